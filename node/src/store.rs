@@ -30,7 +30,6 @@ mod tx_index;
 mod writer;
 
 use std::borrow::Borrow;
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -97,7 +96,8 @@ pub struct StoreSizes {
 #[derive(Debug)]
 pub struct Store {
     tables: Arc<Tables>,
-    writer: Mutex<Writer>,
+    /// `None` in a preview.
+    writer: Option<Mutex<Writer>>,
     path: Option<PathBuf>,
     commits: AtomicU64,
     committed_bytes: AtomicU64,
@@ -132,7 +132,25 @@ impl Store {
         })
     }
 
-    /// Opens an existing store without changing it. Repairs and commits stay in memory.
+    /// Turns the files of a store that was copied while it was open into one durable file. This
+    /// reads only the pages that it changes, so [`verify`](Self::verify) the copy too.
+    pub fn close_copy(path: &Path, identity: &StoreIdentity) -> Result<(), StoreError> {
+        draft::create_or_upgrade(path, identity, &[])?;
+        let damage = FirstDamage::default();
+        damage.catch(|| {
+            let pages = CheckedPages::new(files::open_file(path)?, damage.clone());
+            let tables = migrated(files::open_tables(pages)?, identity, &damage)?;
+            if tables::log_generation(&tables.database)?.is_some() {
+                files::check_log_exists(path)?;
+            }
+            let missing = tables.missing_commits(&files::open_log(path)?)?;
+            tables.write(&missing.unwrap_or_default(), None)?;
+            migrate::raise_schema(&tables)?;
+            files::remove_log(path).map_err(StoreError::from_io)
+        })
+    }
+
+    /// Opens an existing store for reading only. Repairs stay in memory, and a write panics.
     pub fn preview(path: &Path, identity: &StoreIdentity) -> Result<Self, StoreError> {
         Self::preview_after(path, identity, Depth::Bounded)
     }
@@ -149,7 +167,12 @@ impl Store {
     ) -> Result<Self, StoreError> {
         let damage = FirstDamage::default();
         let database = files::check(path, identity, depth, &damage)?;
-        damage.catch(|| Self::resume(database, files::preview_log(path)?, identity, &damage, None))
+        damage.catch(|| {
+            let tables = migrated(database, identity, &damage)?;
+            let missing = tables.missing_commits(&files::preview_log(path)?)?;
+            tables.layers_mut().active = missing.unwrap_or_default();
+            Ok(Self::new(tables, None, None))
+        })
     }
 
     /// Migrates the tables, and adds what a crash has left in the log.
@@ -160,11 +183,14 @@ impl Store {
         damage: &FirstDamage,
         path: Option<PathBuf>,
     ) -> Result<Self, StoreError> {
-        identity::check_identity(&database, identity)?;
-        let tables = Arc::new(Tables::new(database, damage.clone())?);
-        migrate::migrate(&tables)?;
-        let writer = Mutex::new(Writer::resume(Arc::clone(&tables), log)?);
-        Ok(Self { tables, writer, path, commits: 0.into(), committed_bytes: 0.into() })
+        let tables = migrated(database, identity, damage)?;
+        let writer = Writer::resume(Arc::clone(&tables), log)?;
+        Ok(Self::new(tables, Some(writer), path))
+    }
+
+    fn new(tables: Arc<Tables>, writer: Option<Writer>, path: Option<PathBuf>) -> Self {
+        let writer = writer.map(Mutex::new);
+        Self { tables, writer, path, commits: 0.into(), committed_bytes: 0.into() }
     }
 
     /// The store's file, if it has one.
@@ -247,21 +273,34 @@ impl Store {
     }
 
     fn writer(&self) -> MutexGuard<'_, Writer> {
+        let writer = self.writer.as_ref().expect("a preview must not be written");
         // After a panic, the writer refuses all work.
-        self.writer.lock().unwrap_or_else(PoisonError::into_inner)
+        writer.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Drop for Store {
     /// Moves the log to the tables and removes it. If that fails, the log stays as after a crash.
     fn drop(&mut self) {
-        if self.writer().close().is_ok() {
-            for log in self.path.iter().flat_map(|path| log_paths(path)) {
-                // A log that stays is ignored.
-                let _ = fs::remove_file(log);
-            }
+        if self.writer.is_some()
+            && self.writer().close().is_ok()
+            && let Some(path) = &self.path
+        {
+            let _ = files::remove_log(path);
         }
     }
+}
+
+/// The tables of a store that belongs to `identity`, in today's layout.
+fn migrated(
+    database: Database,
+    identity: &StoreIdentity,
+    damage: &FirstDamage,
+) -> Result<Arc<Tables>, StoreError> {
+    identity::check_identity(&database, identity)?;
+    let tables = Tables::new(database, damage.clone())?;
+    migrate::migrate(&tables)?;
+    Ok(Arc::new(tables))
 }
 
 fn decode<R: Wire>(key: &Key, bytes: &[u8]) -> Result<R, StoreError> {

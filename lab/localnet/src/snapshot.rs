@@ -26,10 +26,10 @@ use crate::control::handover;
 use crate::control::{change, faults};
 use crate::description::{self, GENESIS, NodeId};
 use crate::error::LocalnetError;
-use crate::folder::files::remove;
+use crate::folder::files::{remove, sync};
 use crate::folder::names::{IDENTITY_FILE, STORE};
 use crate::folder::snapshots::{
-    self, About, Contents, Draft, FOLDER, Snapshot, copy_file, digest_of, faults_name,
+    self, About, Contents, Draft, FOLDER, Snapshot, copy_unsynced, digest_of, faults_name,
     snapshot_names, store_name,
 };
 use crate::folder::stores;
@@ -220,16 +220,17 @@ async fn copy_state(network: &Network, folder: &Path) -> Result<Contents, Localn
     }
     while_suspended(network, &network.indices(), || {
         for (source, name) in &sources {
-            copy_file(source, &folder.join(name))?;
+            copy_unsynced(source, &folder.join(name))?;
         }
         logs.retain(|(log, _)| log.exists());
-        logs.iter().try_for_each(|(log, copy)| copy_file(log, copy).map(drop))
+        logs.iter().try_for_each(|(log, copy)| copy_unsynced(log, copy))
     })
     .await?;
     stores::close_stores(network, folder)?;
     for (_, name) in sources {
-        let digest = digest_of(&folder.join(&name))?;
-        contents.files.insert(name, digest);
+        let path = folder.join(&name);
+        sync(&path)?;
+        contents.files.insert(name, digest_of(&path)?);
     }
     Ok(contents)
 }
@@ -273,8 +274,8 @@ async fn last_among(
     let mut id = status.tip;
     let mut height = status.height;
     while height > Height::GENESIS && !blocks.contains(&(id, height)) {
-        let block = peer.client.block(BlockRef::Id(id)).await.map_err(|error| peer.error(error))?;
-        id = block.summary.parent;
+        let block = peer.client.block_summary(BlockRef::Id(id)).await;
+        id = block.map_err(|error| peer.error(error))?.summary.parent;
         height = Height(height.0 - 1);
     }
     Ok((id, height))

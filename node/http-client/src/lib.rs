@@ -201,6 +201,11 @@ impl Client {
         self.block_page(block, BlockQuery::default())
     }
 
+    /// `GET /v1/blocks/{block}`, without its transactions.
+    pub fn block_summary(&self, block: BlockRef) -> BoxFuture<'_, Result<BlockInfo, ClientError>> {
+        self.block_page(block, BlockQuery { skip: None, limit: Some(0) })
+    }
+
     /// `GET /v1/blocks/{block}`, with some of its transactions.
     pub fn block_page(
         &self,

@@ -1,7 +1,7 @@
 //! The store's files: their names, how they are opened, and what is checked before.
 
-use std::fs::File;
-use std::io::Read as _;
+use std::fs::{self, File};
+use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
 use redb::backends::{FileBackend, InMemoryBackend};
@@ -10,6 +10,7 @@ use redb::{Builder, Database, StorageBackend};
 use super::damage::FirstDamage;
 use super::hot::HotBytes;
 use super::identity::check_identity;
+use super::layer::Layers;
 use super::log::Log;
 use super::pages::{self, CheckedPages};
 use super::preview::Preview;
@@ -89,14 +90,20 @@ pub(super) fn check(
         }
         check_identity(&database, identity)?;
         if let Some(first) = log_generation(&database)? {
-            if let Some(file) = log_paths(path).iter().position(|log| !log.exists()) {
-                return Err(StoreError::LogMissing { file });
-            }
+            check_log_exists(path)?;
             preview_log(path)?.commits(first, schema(&database)?)?;
         }
-        HotBytes::new(&database)?.try_for_each(|entry| entry.map(drop))?;
+        HotBytes::new(&database, &Layers::default())?.try_for_each(|entry| entry.map(drop))?;
         damage.get().map_or(Ok(database), Err)
     })
+}
+
+/// Checks that a store which was not closed has both files of its log.
+pub(super) fn check_log_exists(path: &Path) -> Result<(), StoreError> {
+    match log_paths(path).iter().position(|log| !log.exists()) {
+        Some(file) => Err(StoreError::LogMissing { file }),
+        None => Ok(()),
+    }
 }
 
 /// Opens the tables in a file that has some.
@@ -113,6 +120,12 @@ pub(super) fn open_log(path: &Path) -> Result<Log, StoreError> {
     let open = |path: PathBuf| open_file(&path).map(|file| Box::new(file) as _);
     let [first, second] = log_paths(path).map(open);
     Log::new([first?, second?])
+}
+
+/// Removes the log of a store whose tables have all commits. If this fails, the next open
+/// ignores the log.
+pub(super) fn remove_log(path: &Path) -> io::Result<()> {
+    log_paths(path).iter().try_for_each(fs::remove_file)
 }
 
 /// The log of the store at `path`. Its changes stay in memory.

@@ -1,6 +1,6 @@
 //! The records that a node reads when it starts.
 
-use std::collections::btree_map;
+use std::collections::{BTreeMap, BTreeSet, btree_map};
 use std::iter::Peekable;
 use std::marker::PhantomData;
 
@@ -12,6 +12,7 @@ use synod_ledger::TxId;
 use synod_machine::{Bytes, Key, Wire};
 use synod_peer::Record;
 
+use super::layer::Layers;
 use super::tables::{RECORDS, RecordKey};
 use super::{Store, StoreError, catch_damage, decode, payment_log, storage};
 
@@ -19,9 +20,11 @@ impl Store {
     /// Iterates over all records in hot keyspaces, which are those below [`Key::COLD`], in the
     /// order of their keys.
     pub fn hot<R: Wire>(&self) -> Result<Hot<R>, StoreError> {
-        self.writer().write_through(&[])?;
-        let bytes = self.tables.damage.catch(|| HotBytes::new(&self.tables.database))?;
-        Ok(Hot { bytes: Some(bytes), record: PhantomData })
+        Ok(Hot { bytes: Some(self.hot_bytes()?), record: PhantomData })
+    }
+
+    pub(super) fn hot_bytes(&self) -> Result<HotBytes, StoreError> {
+        self.tables.damage.catch(|| HotBytes::new(&self.tables.database, &self.tables.layers()))
     }
 
     /// The [hot](Self::hot) records of a node. They are decoded in this crate, which is optimised.
@@ -52,17 +55,24 @@ impl Store {
     }
 
     fn content_keys(&self, keyspace: u8) -> Result<Vec<Key>, StoreError> {
-        self.writer().write_through(&[])?;
         let [first, last] = [0, u8::MAX]
             .map(|byte| synod_peer::content_key(Key::new(keyspace, Bytes([byte; 32]))).to_bytes());
         self.tables.damage.catch(|| {
+            let layers = self.tables.layers();
             let transaction = self.tables.database.begin_read().map_err(storage)?;
             let records = transaction.open_table(RECORDS).map_err(storage)?;
-            let mut keys = Vec::new();
+            let mut keys = BTreeSet::new();
             for entry in records.range_owned::<&[u8; 33]>(&first..=&last).map_err(storage)? {
                 keys.extend(Key::from_bytes(entry.map_err(storage)?.0.value()));
             }
-            Ok(keys)
+            for (key, record) in layers.changes() {
+                if record.is_none() {
+                    keys.remove(key);
+                } else if (first..=last).contains(&key.to_bytes()) {
+                    keys.insert(*key);
+                }
+            }
+            Ok(Vec::from_iter(keys))
         })
     }
 }
@@ -86,21 +96,30 @@ impl<R: Wire> Iterator for Hot<R> {
     }
 }
 
-/// The encoded records of the table and of the transaction log, merged in the order of their keys.
+/// The encoded hot records, in the order of their keys.
 pub(super) struct HotBytes {
     table: Peekable<OwnedRange<RecordKey, &'static [u8]>>,
-    payments: Peekable<btree_map::IntoIter<[u8; 32], Vec<u8>>>,
+    /// The transactions, and the changes that the table lacks. `None` is a deletion.
+    others: Peekable<btree_map::IntoIter<Key, Option<Vec<u8>>>>,
 }
 
 impl HotBytes {
-    pub(super) fn new(database: &impl ReadableDatabase) -> Result<Self, StoreError> {
+    pub(super) fn new(
+        database: &impl ReadableDatabase,
+        layers: &Layers,
+    ) -> Result<Self, StoreError> {
         let transaction = database.begin_read().map_err(storage)?;
-        let cold = Key::new(Key::COLD, Bytes::ZERO).to_bytes();
+        let cold = Key::new(Key::COLD, Bytes::ZERO);
         let records = transaction.open_table(RECORDS).map_err(storage)?;
-        Ok(Self {
-            table: records.range_owned::<&[u8; 33]>(..&cold).map_err(storage)?.peekable(),
-            payments: payment_log::records(&transaction)?.into_iter().peekable(),
-        })
+        let table = records.range_owned::<&[u8; 33]>(..&cold.to_bytes()).map_err(storage)?;
+        let mut others: BTreeMap<_, _> = payment_log::records(&transaction)?
+            .into_iter()
+            .map(|(name, bytes)| (ReplicaRecord::payment_key(TxId(Bytes(name))), Some(bytes)))
+            .collect();
+        for (key, bytes) in layers.changes().filter(|(key, _)| **key < cold) {
+            others.insert(*key, bytes.map(<[u8]>::to_vec));
+        }
+        Ok(Self { table: table.peekable(), others: others.into_iter().peekable() })
     }
 }
 
@@ -108,19 +127,25 @@ impl Iterator for HotBytes {
     type Item = Result<(Key, Vec<u8>), StoreError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        let payment_key = |name: [u8; 32]| ReplicaRecord::payment_key(TxId(Bytes(name)));
-        let payment = self.payments.peek().map(|(name, _)| payment_key(*name).to_bytes());
-        let entry = self.table.next_if(|entry| match (entry, payment) {
-            (Ok((key, _)), Some(payment)) => *key.value() < payment,
-            _ => true,
-        });
-        let Some(entry) = entry else {
-            return self.payments.next().map(|(name, bytes)| Ok((payment_key(name), bytes)));
-        };
-        Some(entry.map_err(storage).map(|(key, bytes)| {
-            let key = Key::from_bytes(key.value())
-                .expect("all keys of the table have the length of an encoded key");
-            (key, bytes.value().to_vec())
-        }))
+        loop {
+            let other = self.others.peek().map(|(key, _)| key.to_bytes());
+            let earlier = self.table.next_if(|entry| match (entry, other) {
+                (Ok((key, _)), Some(other)) => *key.value() < other,
+                _ => true,
+            });
+            if let Some(entry) = earlier {
+                return Some(entry.map_err(storage).map(|(key, bytes)| {
+                    let key = Key::from_bytes(key.value())
+                        .expect("all keys of the table have the length of an encoded key");
+                    (key, bytes.value().to_vec())
+                }));
+            }
+            let (key, bytes) = self.others.next()?;
+            // The table may have an older record of this key.
+            self.table.next_if(|it| it.as_ref().is_ok_and(|it| *it.0.value() == key.to_bytes()));
+            if let Some(bytes) = bytes {
+                return Some(Ok((key, bytes)));
+            }
+        }
     }
 }

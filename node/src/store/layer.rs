@@ -32,6 +32,11 @@ impl Layers {
         self.frozen.as_deref().into_iter().chain([&self.active])
     }
 
+    /// All changes of records. Of two with the same key, the newer comes later.
+    pub(super) fn changes(&self) -> impl Iterator<Item = (&Key, Option<&[u8]>)> {
+        self.oldest_first().flat_map(Layer::records)
+    }
+
     /// The last change of a key: a record, or its deletion.
     pub(super) fn get(&self, key: &Key) -> Option<Option<&[u8]>> {
         self.active.get(key).or_else(|| self.frozen.as_ref()?.get(key))

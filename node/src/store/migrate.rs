@@ -45,6 +45,16 @@ pub(super) fn migrate(tables: &Tables) -> Result<(), StoreError> {
     Ok(())
 }
 
+/// Raises the schema of migrated tables that need no log and will not begin one.
+pub(super) fn raise_schema(tables: &Tables) -> Result<(), StoreError> {
+    if schema(&tables.database)? == SCHEMA {
+        return Ok(());
+    }
+    let transaction = tables.begin()?;
+    identity::write_schema(&transaction)?;
+    transaction.commit().map_err(storage)
+}
+
 fn move_coins(tables: &Tables, transaction: &WriteTransaction) -> Result<(), StoreError> {
     let mut records = transaction.open_table(RECORDS).map_err(storage)?;
     let [first, last] = [0, u8::MAX].map(|byte| coin_key([byte; 32]).to_bytes());

@@ -224,7 +224,7 @@ mod tests {
                 );
             }
             store.writer().write_through(&[]).expect("written");
-            let hot = super::super::hot::HotBytes::new(&store.tables.database).expect("read");
+            let hot = store.hot_bytes().expect("read");
             assert!(hot.map(|record| record.expect("read")).eq(model.clone()), "round {round}");
             assert_eq!(store.sizes().expect("read").records, model.len() as u64);
         }

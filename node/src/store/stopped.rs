@@ -16,7 +16,6 @@ use synod_ledger::{Address, Amount, Block, BlockId, Tx, TxId};
 use synod_machine::{Bytes, Effect, Key, wire};
 use synod_peer::{Record, codec};
 
-use super::hot::HotBytes;
 use super::{FILE, Store, StoreError, StoreIdentity, Write, decode, draft, files};
 use crate::net::Identity;
 use crate::{damage_report, driver};
@@ -174,7 +173,6 @@ impl StoppedStore {
         wait_unlocked(|| open(&self.path(), &self.owner))
     }
 
-    /// Summarises a store that was just opened, so that its tables have all commits.
     fn summarise(&self, store: &Store, is_light: bool) -> Result<StoreSummary, StoreError> {
         let records = chain_records(store)?;
         Ok(StoreSummary::read(&self.chain, is_light, records.into_iter())?)
@@ -203,7 +201,7 @@ const UNLOCK_POLL: Duration = Duration::from_millis(5);
 fn chain_records(store: &Store) -> Result<Vec<(Key, ReplicaRecord)>, StoreError> {
     store.tables.damage.catch(|| {
         let mut records = Vec::new();
-        for entry in HotBytes::new(&store.tables.database)? {
+        for entry in store.hot_bytes()? {
             let (key, bytes) = entry?;
             // After a load, most records are transactions, which say nothing about the chain.
             if !ReplicaRecord::is_payment_key(&key)

@@ -15,6 +15,7 @@ use synod_machine::Key;
 use super::damage::FirstDamage;
 use super::identity::{self, META};
 use super::layer::{Layer, Layers};
+use super::log::Log;
 use super::payment_log::PaymentLog;
 use super::runs::{Labels, MergeTree};
 use super::{StoreError, coins, storage, tx_index};
@@ -60,6 +61,16 @@ impl Tables {
 
     pub(super) fn layers_mut(&self) -> RwLockWriteGuard<'_, Layers> {
         self.layers.write().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The commits that only the log has, or `None` if the store was closed.
+    pub(super) fn missing_commits(&self, log: &Log) -> Result<Option<Layer>, StoreError> {
+        let Some(first) = log_generation(&self.database)? else { return Ok(None) };
+        let mut layer = Layer::default();
+        for commit in log.commits(first, schema(&self.database)?)? {
+            layer.add(commit)?;
+        }
+        Ok(Some(layer))
     }
 
     pub(super) fn begin(&self) -> Result<WriteTransaction, StoreError> {

@@ -226,6 +226,38 @@ fn a_store_that_a_crash_has_left_is_repaired_only_by_its_owner() {
 }
 
 #[test]
+fn a_copy_of_an_open_store_has_its_logged_changes_before_and_after_it_is_closed() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let [path, copy] = ["store.redb", "copy.redb"].map(|name| folder.path().join(name));
+    let store = Store::open(&path, &identity()).expect("created");
+    let in_tables = [1, 2, 3].map(|name| put(key(1, name), name));
+    store.writer().write_through(&in_tables).expect("written");
+    let logged = [put(key(1, 0), 7), put(key(1, 1), 8), Write::Delete { key: key(1, 2) }];
+    store.commit(&logged).expect("committed");
+    fs::copy(&path, &copy).expect("copied");
+    for (log, copy) in log_paths(&path).iter().zip(log_paths(&copy)) {
+        fs::copy(log, copy).expect("copied");
+    }
+    let hot_records = || {
+        let preview = Store::verify(&copy, &identity()).expect("readable");
+        preview.hot().expect("read").collect::<Result<Vec<(Key, Note)>, _>>().expect("read")
+    };
+    let expected = [(key(1, 0), Note(7)), (key(1, 1), Note(8)), (key(1, 3), Note(3))];
+    assert_eq!(hot_records(), expected);
+
+    let [log, _] = log_paths(&copy);
+    let moved = folder.path().join("moved");
+    fs::rename(&log, &moved).expect("renamed");
+    let refusal = Store::close_copy(&copy, &identity());
+    assert!(matches!(refusal, Err(StoreError::LogMissing { file: 0 })));
+    fs::rename(&moved, &log).expect("renamed");
+
+    Store::close_copy(&copy, &identity()).expect("closed");
+    assert!(log_paths(&copy).iter().all(|log| !log.exists()));
+    assert_eq!(hot_records(), expected);
+}
+
+#[test]
 fn stores_of_other_schemas_are_refused_and_not_changed() {
     let (_folder, path) = folder_with_store();
     set_schema(&path, SCHEMA + 1);

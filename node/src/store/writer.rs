@@ -9,7 +9,7 @@ use std::thread::{self, JoinHandle};
 
 use super::layer::Layer;
 use super::log::{FrameId, Log};
-use super::tables::{self, Tables};
+use super::tables::Tables;
 use super::{StoreError, Write};
 
 /// A generation is full with once to twice this many bytes. Memory holds two, and a restart reads
@@ -35,11 +35,7 @@ pub(super) struct Writer {
 impl Writer {
     /// Writes what a crash has left in the log to the tables, and begins a new log.
     pub(super) fn resume(tables: Arc<Tables>, mut log: Log) -> Result<Self, StoreError> {
-        if let Some(first) = tables::log_generation(&tables.database)? {
-            let mut layer = Layer::default();
-            for commit in log.commits(first, tables::schema(&tables.database)?)? {
-                layer.add(commit)?;
-            }
+        if let Some(layer) = tables.missing_commits(&log)? {
             tables.write(&layer, None)?;
         }
         synod_crash::point("store/log-replayed");

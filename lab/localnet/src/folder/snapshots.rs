@@ -142,6 +142,13 @@ pub(crate) fn copy_file(from: &Path, to: &Path) -> Result<Bytes<32>, LocalnetErr
     Ok(digest)
 }
 
+/// Copies a file without a sync. The file system may share the data between both.
+pub(crate) fn copy_unsynced(from: &Path, to: &Path) -> Result<(), LocalnetError> {
+    let mut source = open_regular(from).map_err(|error| LocalnetError::io(from, error))?;
+    let copied = File::create(to).and_then(|mut copy| io::copy(&mut source, &mut copy));
+    copied.map(drop).map_err(|error| LocalnetError::io(to, error))
+}
+
 /// Writes the file `from` to `copy`, and returns its SHA-256. `to` names the copy in errors.
 fn copy_to(from: &Path, copy: &mut impl io::Write, to: &Path) -> Result<Bytes<32>, LocalnetError> {
     let unread = |error| LocalnetError::io(from, error);

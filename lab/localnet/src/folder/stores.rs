@@ -13,7 +13,7 @@ use synod_machine::{Bytes, Key};
 use synod_node::api::DROPPED;
 use synod_node::config::{load_genesis, stake_key};
 use synod_node::net::public_key_of;
-use synod_node::store::{Store, StoreError, StoreIdentity, Write, log_paths, wait_unlocked};
+use synod_node::store::{Store, StoreError, StoreIdentity, Write, wait_unlocked};
 use synod_peer::{Record, codec};
 
 use crate::description::NodeId;
@@ -37,16 +37,13 @@ pub(crate) fn verify_stores(
     Ok(blocks)
 }
 
-/// Opens and closes the copied stores in `dir`, so that each is one file without a log.
+/// Makes each copied store in `dir` one durable file without a log.
 pub(crate) fn close_stores(folder: &Folder, dir: &Path) -> Result<(), LocalnetError> {
-    stores_in(folder, dir).into_iter().try_for_each(|(index, path)| {
-        drop(open_store(folder, index, path.clone(), Store::open)?);
-        if log_paths(&path).iter().any(|log| log.exists()) {
-            let what = format!("{} cannot be written; is the disk full?", path.display());
-            return Err(LocalnetError::Check { what });
-        }
-        Ok(())
-    })
+    for (index, path) in stores_in(folder, dir) {
+        let owner = store_owner(folder, index)?;
+        Store::close_copy(&path, &owner).map_err(|error| failure(&path, &error))?;
+    }
+    Ok(())
 }
 
 /// Returns the transactions and files that a revert to the snapshot in `dir` drops. Each block that

@@ -127,7 +127,8 @@ pub(super) async fn mine_at_any(
     let mut refusal = None;
     for peer in makers {
         if let Some(parent) = request.parent {
-            let has_parent = async || Ok(peer.client.block(BlockRef::Id(parent)).await.is_ok());
+            let has_parent =
+                async || Ok(peer.client.block_summary(BlockRef::Id(parent)).await.is_ok());
             side.wait(peer, "the parent of the next block", has_parent).await?;
         }
         match peer.client.mine(request).await {

@@ -63,7 +63,7 @@ impl ReachablePeer {
 
     /// Whether a block is on the node's main chain.
     pub(crate) async fn has_followed(&self, id: BlockId) -> Result<bool, LocalnetError> {
-        match self.client.block(BlockRef::Id(id)).await {
+        match self.client.block_summary(BlockRef::Id(id)).await {
             Ok(block) => Ok(block.active),
             Err(ClientError::Api(error)) if error.status == 404 => Ok(false),
             // A node reports a block as pruned only if the block is on its main chain.

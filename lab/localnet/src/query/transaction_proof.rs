@@ -72,7 +72,7 @@ impl ReachablePeer {
         match self.client.headers(block).await?.first() {
             Some(header) => Ok(header.root),
             // The node answers for the block with the reason why it has no header.
-            None => Ok(self.client.block(block).await?.root),
+            None => Ok(self.client.block_summary(block).await?.root),
         }
     }
 }

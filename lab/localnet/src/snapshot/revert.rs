@@ -85,9 +85,7 @@ pub async fn revert(
     let pending = pending(network).await;
     let mut running = network.indices();
     running.retain(|index| network.state(*index) != PeerState::Stopped);
-    for &index in &running {
-        network.kill(index).await?;
-    }
+    network.kill_all(&running).await?;
     synod_crash::point("revert/nodes-killed");
     let reopened = Loans::of(network.dir()).reopen();
     let dropped =
