@@ -1,12 +1,14 @@
-//! Waits until nodes are connected to each other and have the same tip.
+//! Waits until nodes are connected to each other and agree on a tip.
+
+mod tips;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures::future::join_all;
-use synod_ledger::{BlockId, Height};
 use synod_node::api::types::{ConnectedPeer, ConnectionRole, Faults, Status};
 
+use self::tips::{Tip, TipWatch};
 use crate::description::NodeId;
 use crate::error::LocalnetError;
 use crate::folder::fault_files;
@@ -20,8 +22,7 @@ use crate::query::{conflicts, processes};
 pub struct Connectivity {
     /// The number of nodes that have enough connections and a settled tip.
     pub connected: usize,
-    /// Whether all nodes have the same tip, or tips of equal weight in a devnet, and report no
-    /// conflicting commits.
+    /// Whether all nodes agree on a tip, and report no conflicting commits.
     pub agree: bool,
 }
 
@@ -44,28 +45,9 @@ pub async fn wait_connected(
     };
     let connections_min =
         |index| partition::linked(network.nodes(), &cuts, index).take(needed(index)).count();
-    // Only the next block breaks a tie, and a devnet makes blocks only on demand.
-    let description = network.description();
-    let allows_ties = description.is_on_demand() && description.validators.is_empty();
-    let is_final = description.chain.consensus.about().is_final();
-    let mut first_height = None;
+    let mut tips = TipWatch::of(network.description());
     loop {
         let peers = join_all(indices.iter().map(|&index| connections(network, index))).await;
-        let heights = peers.iter().map(|peer| Some(peer.tip.as_ref()?.height));
-        let heights: Option<Vec<Height>> = heights.collect();
-        first_height = first_height.or(heights.and_then(|all| all.into_iter().max()));
-        // Some tips need only reach the height seen at the start. A light client learns of blocks
-        // some seconds late, so a fast chain is always ahead of it. And under load, blocks become
-        // final faster than all nodes can answer.
-        let has_caught_up = |tip: &Tip| first_height.is_some_and(|first| tip.height >= first);
-        let is_same = |(one, other): (&Tip, &Tip)| {
-            one.id == other.id
-                || allows_ties && one.work == other.work
-                || one.is_light && has_caught_up(one)
-                || is_final
-                    && one.height != other.height
-                    && [one, other].into_iter().all(has_caught_up)
-        };
         let is_connected = |peer: &&Connections| {
             peer.others.len() >= connections_min(peer.index) && peer.tip.is_some()
         };
@@ -73,17 +55,19 @@ pub async fn wait_connected(
         let members = |side: &Vec<NodeId>| -> Vec<&Connections> {
             peers.iter().filter(|peer| side.contains(&peer.index)).collect()
         };
-        let agree = sides.iter().map(members).all(|side| {
-            let first = side[0].tip.as_ref();
-            side.iter().all(|peer| peer.tip.as_ref().zip(first).is_some_and(is_same))
-        });
+        let is_whole =
+            connected == indices.len() && sides.iter().all(|side| is_one_network(&members(side)));
+        let seen = peers.iter().filter_map(|peer| Some((peer.index, peer.tip.clone()?))).collect();
+        let agree = tips.observe(&sides, &seen);
+        if !is_whole {
+            tips.forget();
+        }
         // Waiting would not end a conflict, so it is only reported.
         let statuses = || peers.iter().filter_map(|peer| peer.status.as_ref());
         let is_forked = statuses().any(|status| status.violation.is_some())
             || conflicts::find(statuses()).is_some();
         on_change(Connectivity { connected, agree: agree && !is_forked });
-        let are_sides_whole = || sides.iter().all(|side| is_one_network(&members(side)));
-        if connected == indices.len() && (agree || is_forked) && are_sides_whole() {
+        if is_whole && (agree || is_forked) {
             return Ok(());
         }
         if !poll.again().await {
@@ -165,12 +149,7 @@ async fn connections(network: &Network, index: NodeId) -> Connections {
     let status = status.ok();
     let mut others = others.unwrap_or_default();
     others.retain(|other| other.role != ConnectionRole::Overlay);
-    let tip = status.as_ref().filter(|status| status.settled).map(|status| Tip {
-        id: status.tip,
-        height: status.height,
-        work: status.work.clone(),
-        is_light: status.light,
-    });
+    let tip = status.as_ref().filter(|status| status.settled).map(Tip::of);
     Connections { index, peer_id: network.nodes()[index].peer_id.clone(), others, tip, status }
 }
 
@@ -182,13 +161,6 @@ struct Connections {
     /// `None` while the node does not answer or is changing its tip.
     tip: Option<Tip>,
     status: Option<Status>,
-}
-
-struct Tip {
-    id: BlockId,
-    height: Height,
-    work: String,
-    is_light: bool,
 }
 
 /// The minimum number of connections of each node. A random graph in which each node has three
