@@ -10,8 +10,6 @@ import json
 import math
 import os
 import re
-import socket
-import ssl
 import threading
 import time
 import weakref
@@ -21,6 +19,8 @@ from dataclasses import dataclass
 from email.utils import parsedate_to_datetime
 from typing import Any
 from urllib.parse import urlsplit
+
+from .connection import Connection, Response, Timeout
 
 CONNECTION_ERRORS = (OSError, http.client.HTTPException)
 """The errors of a connection that is refused, breaks, or stays silent."""
@@ -103,59 +103,45 @@ class Transport:
         """Yields the bytes of an event stream. Fails if the connection stays silent, or when the
         caller has no `time_left`, which is asked before each read."""
         silence_max = min(self.timeout, SILENCE_MAX)
-        deadline = time.monotonic() + min(silence_max, time_left())
+
+        def timeout() -> float | None:
+            return _as_timeout(min(silence_max, time_left()))
+
         pid = os.getpid()
-        with closing(self._connect(deadline)) as connection:
-            sock = connection.sock
-            with self._send(connection, Request("GET", path)) as response:
-                kind = response.getheader("content-type", "text/event-stream")
-                if response.status != 200 or not kind.startswith("text/event-stream"):
-                    _read_answer(response, sock, deadline)
-                    raise _foreign(response.status)
-                while not response.isclosed():
-                    seconds = min(silence_max, time_left())
-                    if seconds <= 0:
-                        raise TimeoutError("timed out")
-                    sock.settimeout(seconds)
-                    part = response.read1(PART_BYTES)
-                    if not part:
-                        return
-                    yield part
-                    if os.getpid() != pid:
-                        raise ConnectionAbortedError("the stream belongs to the parent process")
+        with closing(Connection(self._url, timeout())) as connection:
+            response = self._send(connection, Request("GET", path), timeout)
+            kind = response.headers.get("content-type", "text/event-stream")
+            if response.status != 200 or not kind.startswith("text/event-stream"):
+                _read_answer(response)
+                raise _foreign(response.status)
+            for part in response.body:
+                yield part
+                if os.getpid() != pid:
+                    raise ConnectionAbortedError("the stream belongs to the parent process")
 
     def _attempt(self, request: Request, deadline: float) -> Any:
-        idle: _Idle | None = vars(self._local).pop("idle", None)
-        connection = (idle and idle.take()) or self._connect(deadline)
+        def timeout() -> float | None:
+            return _as_timeout(deadline - time.monotonic())
+
+        kept: _Kept | None = vars(self._local).pop("kept", None)
+        if not (kept and kept.is_usable()):
+            kept = _Kept(Connection(self._url, timeout()))
         try:
-            sock = connection.sock
-            sock.settimeout(_time_left(deadline))
-            with self._send(connection, request) as response:
-                answer = _read_answer(response, sock, deadline)
+            return _read_answer(self._send(kept.connection, request, timeout))
         except BaseException as error:
             # After a refusal, the connection is still in step with the node.
-            if isinstance(error, ApiError):
-                self._local.idle = _Idle(connection)
-            else:
-                connection.close()
+            if not isinstance(error, ApiError):
+                kept.close()
             raise
-        self._local.idle = _Idle(connection)
-        return answer
+        finally:
+            kept.used_at = time.monotonic()
+            self._local.kept = kept
 
-    def _connect(self, deadline: float) -> http.client.HTTPConnection:
-        is_secure = self._url.scheme == "https"
-        kind = http.client.HTTPSConnection if is_secure else http.client.HTTPConnection
-        connection = kind(self._url.netloc, timeout=_time_left(deadline))
-        connection.connect()
-        return connection
-
-    def _send(
-        self, connection: http.client.HTTPConnection, request: Request
-    ) -> http.client.HTTPResponse:
+    def _send(self, connection: Connection, request: Request, timeout: Timeout) -> Response:
         headers = self._headers | ({"content-type": "application/json"} if request.body else {})
         path = self._url.path.rstrip("/") + request.path
-        connection.request(request.method, path, request.body, headers)
-        return connection.getresponse()
+        body = (request.body or "").encode()
+        return connection.request(request.method, path, headers, body, timeout)
 
 
 def is_temporary(error: ApiError) -> bool:
@@ -169,56 +155,37 @@ def _was_not_examined(error: ApiError) -> bool:
     return error.status == 429 or error.code in ("indexing", "unsettled")
 
 
-class _Idle:
-    """A connection between two requests. It is closed with this object, unless it was taken."""
+class _Kept:
+    """A connection that is kept between requests. It is closed with this object."""
 
-    def __init__(self, connection: http.client.HTTPConnection) -> None:
-        self._connection = connection
+    def __init__(self, connection: Connection) -> None:
+        self.connection = connection
+        self.close = weakref.finalize(self, connection.close)
+        self.used_at = time.monotonic()
         self._pid = os.getpid()
-        self._since = time.monotonic()
-        self._close = weakref.finalize(self, connection.close)
 
-    def take(self) -> http.client.HTTPConnection | None:
-        """The connection, unless it is old, another process opened it, or the node closed it."""
-        sock = self._connection.sock
-        if not sock or self._pid != os.getpid() or time.monotonic() - self._since > IDLE_MAX:
-            return None
-        # Only an open connection has nothing to read. `select` could tell that too, but it takes
-        # no file descriptors above 1,023.
-        sock.setblocking(False)
-        try:
-            sock.recv(1)
-        except (BlockingIOError, ssl.SSLWantReadError):
-            self._close.detach()
-            return self._connection
-        except OSError:
-            pass
-        return None
+    def is_usable(self) -> bool:
+        """False if it is closed or old, or if another process has opened it."""
+        is_own = self.close.alive and self._pid == os.getpid()
+        is_recent = time.monotonic() - self.used_at <= IDLE_MAX
+        return is_own and is_recent and self.connection.is_reusable()
 
 
 def _authorization(token: str | None) -> dict[str, str]:
     token = (os.environ.get("SYNOD_API_TOKEN", "") if token is None else token).strip()
-    # The error of `http.client` for such a header would quote the token.
     if not re.fullmatch(r"[ -~]*", token):
         raise ValueError("the token has characters that cannot be sent; copy it from api.token")
     return {"authorization": f"Bearer {token}"} if token else {}
 
 
-def _time_left(deadline: float) -> float | None:
-    return None if deadline == math.inf else max(deadline - time.monotonic(), 0.001)
+def _as_timeout(seconds_left: float) -> float | None:
+    if seconds_left <= 0:
+        raise TimeoutError("timed out")
+    return None if seconds_left == math.inf else seconds_left
 
 
-def _read_answer(response: http.client.HTTPResponse, sock: socket.socket, deadline: float) -> Any:
-    content = bytearray()
-    while not response.isclosed() and response.length != 0:
-        if time.monotonic() > deadline:
-            raise TimeoutError("timed out")
-        sock.settimeout(_time_left(deadline))
-        content += response.read1(PART_BYTES)
-    # `http.client` takes the end of a connection for the end of the headers or the body.
-    has_no_length = response.length is None and not response.chunked
-    if response.length or (has_no_length and not content):
-        raise http.client.IncompleteRead(bytes(content), response.length)
+def _read_answer(response: Response) -> Any:
+    content = b"".join(response.body)
     if response.status < 300:
         return json.loads(content) if content else None
     try:
@@ -226,7 +193,7 @@ def _read_answer(response: http.client.HTTPResponse, sock: socket.socket, deadli
         error = ApiError(response.status, detail["code"], detail["message"], detail.get("hint"))
     except (KeyError, TypeError, ValueError):
         error = _foreign(response.status)
-    error.retry_after = _retry_after(response.getheader("retry-after", ""))
+    error.retry_after = _retry_after(response.headers.get("retry-after", ""))
     raise error
 
 
@@ -253,4 +220,3 @@ IDLE_MAX = 4.0
 """The seconds for which an unused connection is trusted, as in Node.js. A node allows 30."""
 SILENCE_MAX = 25.0
 """The seconds after which a silent stream is half-open. A node sends a comment every ten."""
-PART_BYTES = 1 << 16

@@ -26,7 +26,7 @@ def test_a_child_opens_its_own_connection(synod_network: Network) -> None:
 
     def port() -> int:
         node.status()
-        return node._transport._local.idle._connection.sock.getsockname()[1]
+        return node._transport._local.kept.connection.sock.getsockname()[1]
 
     parents = port()
     assert in_child(lambda: port() != parents)

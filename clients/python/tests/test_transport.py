@@ -43,6 +43,36 @@ def test_an_answer_may_be_cut_at_any_byte(mock: Mock, monkeypatch: pytest.Monkey
 
 
 @pytest.mark.parametrize(
+    "answer",
+    [
+        b'HTTP/1.1 200 OK\r\nTransfer-Encoding: Chunked\r\n\r\n3;a=b\r\n{"h\r\n'
+        b'B\r\neight":  3}\r\n0\r\ntrailer: 1\r\n\r\n',
+        b'HTTP/1.0 200 OK\r\n\r\n{"height": 3}',
+        b"HTTP/1.1 103 Early Hints\r\n\r\n" + STATUS,
+    ],
+)
+def test_a_proxy_may_frame_an_answer_in_other_ways(mock: Mock, answer: bytes) -> None:
+    mock.play(answer)
+    assert Node(mock.address).height() == 3
+    assert len(mock.received) == 1
+
+
+@pytest.mark.parametrize("answer", [b"HTTP/1.1 200 OK\r\n\r\n", b"SSH-2.0\r\n" + Mock.SILENCE])
+def test_what_is_no_whole_answer_is_an_error(mock: Mock, answer: bytes) -> None:
+    mock.play(answer)
+    with pytest.raises(HTTPException):
+        Node(mock.address).status()
+
+
+@pytest.mark.parametrize("path", ["/a b", "/a HTTP/1.1\r\nx: y", "/é"])
+def test_a_path_cannot_add_a_header(mock: Mock, path: str) -> None:
+    mock.play(STATUS)
+    with pytest.raises(HTTPException):
+        Node(mock.address).get(path)
+    assert not any(mock.lines)
+
+
+@pytest.mark.parametrize(
     ("answer", "code"),
     [
         (Mock.refusal(503, "halted"), "halted"),
