@@ -68,6 +68,7 @@ fn a_users_own_gasper_replaces_ours_and_its_network_never_runs_ours() {
     // Ours has no timeout.
     net.run(&[&own, "up", "--detach", "--nodes=1", "--consensus=gasper", "--param=timeout_ms=900"]);
     net.run(&["down"]);
+    assert_eq!(net.run(&["down"])["stopped"], serde_json::json!([]));
     let refusal = synod_in(&net.dir(), &["up", "--detach"]).stderr;
     let refusal = String::from_utf8_lossy(&refusal);
     assert!(refusal.contains("needs the protocol `gasper`"), "{refusal}");

@@ -102,6 +102,8 @@ pub async fn stop_in(dir: &Path, program: &Path) -> Result<StoppedPeers, Localne
     add_names(&mut stopped.stopped, &remaining);
     add_names(&mut stopped.killed, &killed);
     match opened {
+        // A network stops without its protocol.
+        Err(LocalnetError::Protocol(_)) => Ok(stopped),
         Err(error) if stopped.stopped.is_empty() => Err(error),
         Ok(_) | Err(_) => Ok(stopped),
     }
