@@ -14,7 +14,8 @@ from .timings import Timings
 COMMANDS = {
     "sim run pow-speed --seed {seed} --set peers={size}": 300,
     "sim run pow-speed --seed {seed} --set peers=100 --set stop.blocks={size}": 300,
-    "sim run pow-speed --seed {seed} --set peers={size} --trace trace{size}.json": 30,
+    "sim run pow-speed --seed {seed} --set peers=30 --set stop.blocks={size} "
+    "--trace {size}.json": 30,
     "swarm --consensus pow --first-seed {seed} --seeds {size}": 3,
     "swarm --consensus pbft --first-seed {seed} --seeds {size}": 3,
     "attack double-spend --sim --seed {seed} --runs {size} --runs-max {size}": 200,
@@ -38,8 +39,9 @@ def compare(timings: Timings, _seed: int) -> None:
     """Runs each built-in comparison once, with the seeds of its file."""
     with tempfile.TemporaryDirectory(prefix="synod-features-") as name:
         for file in sorted(COMPARISONS.glob("*.toml")):
-            line = f"compare {file.stem}"
-            timings.record(line, "command", command(line, Path(name)))
+            if not file.stem.endswith("-real"):
+                line = f"compare {file.stem}"
+                timings.record(line, "command", command(line, Path(name)))
 
 
 COMPARISONS = Path(__file__).resolve().parents[3] / "lab" / "experiment" / "presets"

@@ -14,7 +14,7 @@ def read(name: str, page: Path = RESULTS) -> str:
 
 def commit(name: str) -> str | None:
     """The commit at which the page says that a part was measured."""
-    found = re.search(r"^(?:Measured|Simulated) at commit ([^\s,.]+)", read(name), re.MULTILINE)
+    found = re.search(r"(?:Measured|Simulated)\s+at\s+commit\s+([^\s,.]+)", read(name))
     return found[1] if found else None
 
 
