@@ -90,8 +90,8 @@ pub struct Experiment {
     /// so that the window holds whole ones. A window that an axis sets by its values stays.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub whole_epochs: bool,
-    /// Lengthens them in the same way where blocks are never final, so that the window holds this
-    /// many block times.
+    /// Lengthens the warm-up, the window and the time after it where blocks are never final, so
+    /// that the window holds at least this many block times.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub blocks_min: Option<u32>,
     /// The probability that a confidence interval misses the true value: 0.05 for intervals of

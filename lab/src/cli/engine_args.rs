@@ -24,7 +24,7 @@ pub(super) struct EngineArgs {
     /// With pos: the source of randomness that chooses the next block producer [default: epoch]
     #[arg(long, value_parser = choices::lottery(), help_heading = "Consensus")]
     pub(super) lottery: Option<Lottery>,
-    /// Disable slashing: with pos, signing two blocks of one slot costs no stake
+    /// Disable slashing: with pos, signing two blocks of one height costs no stake
     #[arg(long, help_heading = "Consensus")]
     pub(super) no_slasher: bool,
     /// Set a parameter of the engine, such as timeout_ms=500 for jolteon; can be repeated.

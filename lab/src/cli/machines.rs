@@ -117,7 +117,7 @@ pub(super) fn warn_of(uncollected: &[Uncollected]) {
     for Uncollected { machine, peers, reason, .. } in uncollected {
         let text = format!(
             "machine {machine} has not returned the stores and logs of {} ({reason}); they may \
-             still run there. `down` or `up` collects them once it is back. Until then, leave it \
+             still run there. `synod down` collects them once it is back. Until then, leave it \
              out of the hosts; if it is lost for good, use `synod up --abandon {machine}`",
             peers.join(", ")
         );

@@ -15,7 +15,7 @@ use crate::shell::Shell;
 /// The option that asks for a trace.
 #[derive(Debug, Args)]
 pub(super) struct TraceArg {
-    /// Show how it spreads: when each node gets it, from whom, and the duplicates
+    /// Trace the gossip: show arrival times, senders and duplicates
     #[arg(long)]
     pub(super) trace: bool,
 }

@@ -485,7 +485,7 @@ fn in_block(
         },
         Some(at) => {
             let tx = block.payments().get(at)?;
-            let amounts = opened.spent_by(at).filter(|_| is_confirmed);
+            let amounts = if is_confirmed { opened.spent_by(at) } else { None };
             with_amounts(conflicted(tx), tx, amounts.unwrap_or_default())
         }
     };

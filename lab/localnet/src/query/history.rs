@@ -165,7 +165,7 @@ fn entry(listed: HistoryEntry, tip: Height) -> Entry {
         confirmations: height.map_or(0, |height| tip.0 - height.0 + 1),
         amount: if height.is_some() { listed.amount } else { 0 },
         unconfirmed_amount: height.is_none().then_some(listed.amount),
-        fee: listed.fee.filter(|_| kind != Kind::Received),
+        fee: if kind == Kind::Received { None } else { listed.fee },
         others: listed.others,
     }
 }

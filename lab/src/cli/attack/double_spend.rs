@@ -47,9 +47,9 @@ Example:
 
 With proof of work, the attacker is an additional node. With stake or validators, it is some of the
 nodes. A network with validators is copied for each attack, because a fork of final blocks halts it.
-Only the network in --dir is attacked, and all its nodes must listen on loopback. The exit
-code is 0 if all attacks ended, successful or not. With --sim it is 5 if the results disagree with
-theory. docs/how-to/mount-attacks.md describes the strategies.")]
+Only the network in --dir is attacked. Its nodes must listen on loopback or on its own machines.
+The exit code is 0 if all attacks ended, successful or not. With --sim it is 5 if the results
+disagree with theory. docs/how-to/mount-attacks.md describes the strategies.")]
 pub(in crate::cli) struct DoubleSpendArgs {
     /// The strategy of the attack [default: majority against pow and pos, twins where blocks are
     /// final at once, and else partition]

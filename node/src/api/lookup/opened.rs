@@ -1,5 +1,5 @@
-//! Blocks that are prepared for lookups. Whoever has sent many transactions looks many of one block
-//! up, and the block is read and hashed only for the first.
+//! A cache of blocks with their Merkle trees. Clients often look up many transactions of one block,
+//! which is then read and hashed only once.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
