@@ -230,7 +230,7 @@ fn a_copy_of_an_open_store_has_its_logged_changes_before_and_after_it_is_closed(
     let folder = tempfile::tempdir().expect("a temporary folder");
     let [path, copy] = ["store.redb", "copy.redb"].map(|name| folder.path().join(name));
     let store = Store::open(&path, &identity()).expect("created");
-    let in_tables = [1, 2, 3].map(|name| put(key(1, name), name));
+    let in_tables = [1, 2, 3].map(|name| put(key(1, name), name.into()));
     store.writer().write_through(&in_tables).expect("written");
     let logged = [put(key(1, 0), 7), put(key(1, 1), 8), Write::Delete { key: key(1, 2) }];
     store.commit(&logged).expect("committed");
