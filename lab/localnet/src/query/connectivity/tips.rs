@@ -85,7 +85,7 @@ mod tests {
 
     use super::*;
 
-    /// Whether three nodes agree after a poll in which they have these tips. A higher one is better.
+    /// Whether three nodes agree after a poll that shows these tips, of which higher is better.
     fn observe(watch: &mut TipWatch, heights: [u8; 3]) -> bool {
         let tip = |height: u8| Tip {
             id: BlockId(Bytes([height; 32])),
