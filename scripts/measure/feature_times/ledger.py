@@ -167,7 +167,7 @@ class Ledger:
             ("fault restart peer1", self.size),
             ("reorg --depth 1", self.size),
             ("mine 1000", self.size),
-            ("fund bob 1", 1),
+            ("fund bob 1", self.size),
             ("time forward 1h", 1),
             ("node add", self.size),
             ("switch pos", self.size),
