@@ -29,7 +29,7 @@ jobs:
           sudo apt-get update
           sudo apt-get install --yes binutils-aarch64-linux-gnu
       - run: scripts/dist packages
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with:
           name: packages
           path: packages/
@@ -48,7 +48,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v7
         with:
           name: packages
           path: packages
@@ -60,19 +60,21 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v7
         with:
           name: packages
           path: packages
-      - name: Attach the packages to the release
+      - name: Attach the packages, and publish the release
         env:
           GH_REPO: ${{ github.repository }}
           GH_TOKEN: ${{ github.token }}
           NOTES: >-
             Packages for Linux on x86-64 and aarch64. See docs/how-to/install.md to install them,
             and CHANGELOG.md for what has changed.
+        # A published release may be immutable, so it stays a draft until it has its files.
         run: |
           if ! gh release view "$GITHUB_REF_NAME" >/dev/null; then
-            gh release create "$GITHUB_REF_NAME" --verify-tag --notes "$NOTES"
+            gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes "$NOTES"
           fi
           gh release upload "$GITHUB_REF_NAME" --clobber packages/*
+          gh release edit "$GITHUB_REF_NAME" --draft=false
